@@ -59,7 +59,11 @@ Tag %d of DescribeCluster is the envelope for new status and operations. It hold
 |---|---|
 `, wire.TagEnvelope)
 	for _, name := range slices.Sorted(maps.Keys(envelope.Operations)) {
-		fmt.Fprintf(&b, "| %s | %s cluster |\n", name, envelope.Operations[name].Needs)
+		resource := "cluster"
+		if envelope.Operations[name].PerTopic {
+			resource = "topic"
+		}
+		fmt.Fprintf(&b, "| %s | %s %s |\n", name, envelope.Operations[name].Needs, resource)
 	}
 	b.WriteString("\nThe other tags need the permissions of their API. Integers are big-endian.\n\n| API | tag | content |\n|---|---|---|\n")
 	for _, t := range releasedTags {

@@ -59,8 +59,6 @@ func (p *Partition) Mirror(epoch int32) (*Copy, error) {
 // CopyState describes the log of a Copy.
 type CopyState struct {
 	Start, End, HighWatermark, LastStable int64
-	// PurgeOffset is that of storage.Log.
-	PurgeOffset int64
 	// LastEpoch is the leader epoch of the last record, and CommittedEpoch that of the last committed record.
 	// Each is -1 if the log has no such record.
 	LastEpoch, CommittedEpoch int32
@@ -69,7 +67,7 @@ type CopyState struct {
 // State returns the current offsets and leader epochs of the log. It does no I/O. Unlike the other methods of
 // Copy, it may be called from any goroutine.
 func (c *Copy) State() CopyState {
-	s := CopyState{Start: c.log.Start(), PurgeOffset: c.log.PurgeOffset(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
+	s := CopyState{Start: c.log.Start(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
 	s.HighWatermark, s.LastStable = c.partition.watermarks(c.log)
 	s.End = c.log.End()
 	if s.HighWatermark > s.Start {

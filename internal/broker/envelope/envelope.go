@@ -80,6 +80,8 @@ const storeLimit = 15 * time.Minute
 // Operation is a row of Operations.
 type Operation struct {
 	Needs acl.Operation // on the cluster
+	// PerTopic means that the operation needs nothing on the cluster. It omits the topics on which the client lacks Needs.
+	PerTopic bool
 	// Limit, if it is set, replaces the broker's time limit for a request.
 	Limit time.Duration
 	// handle may block until the call's context ends.
@@ -112,6 +114,7 @@ var Operations = map[string]Operation{
 	"release_backup":    {Needs: acl.Alter, handle: (*Server).releaseBackup},
 
 	"delete_cluster_backups": {Needs: acl.Alter, handle: (*Server).deleteClusterBackups, Limit: storeLimit},
+	"list_restored_states":   {Needs: acl.Describe, PerTopic: true, handle: (*Server).listRestoredStates, local: true},
 
 	"create_mirror":     {Needs: acl.Alter, handle: (*Server).createMirror, timeout: mirrorTimeout},
 	"alter_mirror":      {Needs: acl.Alter, handle: (*Server).alterMirror, timeout: mirrorTimeout},
@@ -132,8 +135,10 @@ func (s *Server) Serve(ctx context.Context, c Call, req *adminv1.Request) (*admi
 	if !known {
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "this node does not support the operation; upgrade it")
 	}
-	if err := c.Authorize(op.Needs, acl.Cluster, acl.ClusterName); err != nil {
-		return nil, err
+	if !op.PerTopic {
+		if err := c.Authorize(op.Needs, acl.Cluster, acl.ClusterName); err != nil {
+			return nil, err
+		}
 	}
 	if timeout := cmp.Or(wire.OperationTimeout(req), op.timeout); timeout > 0 {
 		var cancel context.CancelFunc

@@ -74,7 +74,7 @@ func omitDeniedGroups(c *call, result *adminv1.RestoreTopicResponse) {
 }
 
 // describeRestores returns the topics that are being restored or copied, or whose retention is still paused.
-func (s *Server) describeRestores(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+func (s *Server) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
 	result, now := &adminv1.DescribeRestoresResponse{}, s.Clock.NowMillis()
 	for t := range s.Image().Topics() {
 		if t.Restore == nil || s.Restores == nil || !c.Allowed(acl.Describe, acl.Topic, t.Name) {
@@ -86,13 +86,11 @@ func (s *Server) describeRestores(c *call, req *adminv1.Request) (*adminv1.Respo
 		}
 	}
 	slices.SortFunc(result.Topics, func(a, b *adminv1.TopicRestore) int { return strings.Compare(a.GetTopic(), b.GetTopic()) })
-	if req.GetDescribeRestores().GetStates() {
-		result.States = s.listRestoredStates(c)
-	}
 	return &adminv1.Response{Result: &adminv1.Response_DescribeRestores{DescribeRestores: result}}, nil
 }
 
-func (s *Server) listRestoredStates(c *call) (list []*adminv1.RestoredState) {
+func (s *Server) listRestoredStates(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
+	var list []*adminv1.RestoredState
 	for t := range s.Image().Topics() {
 		var barriers []*clusterv1.MirrorBarrier
 		for _, p := range t.Partitions {
@@ -111,7 +109,7 @@ func (s *Server) listRestoredStates(c *call) (list []*adminv1.RestoredState) {
 			list = append(list, &adminv1.RestoredState{Topic: t.Name, TopicId: t.ID[:], Barriers: barriers, RetainUntilMs: until})
 		}
 	}
-	return list
+	return &adminv1.Response{Result: &adminv1.Response_ListRestoredStates{ListRestoredStates: &adminv1.ListRestoredStatesResponse{States: list}}}, nil
 }
 
 // skipLost records the operator's consent to the loss of records. It stops at the first partition that it rejects.

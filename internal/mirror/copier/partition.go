@@ -252,7 +252,7 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	p.progress.Commit(log.HighWatermark)
 	s := &mirrorv1.PartitionStatus{
 		TopicId: p.topic[:], Index: p.index, LeaderEpoch: p.epoch,
-		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch, PurgeOffset: log.PurgeOffset,
+		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch,
 		LastStable: min(log.LastStable, p.progress.Whole(log.HighWatermark)),
 		SourceEnd:  p.progress.SourceEnd, SyncedMs: p.progress.Proven().Millis, FetchedMs: p.fetched, Unaudited: p.progress.Unaudited > 0,
 	}

@@ -143,7 +143,7 @@ func (p *pass) omittedReversal() bool {
 	})
 }
 
-// purgedTopics returns the topics in which a copy has deleted records, or has purged tombstones, whose results may not be copied yet.
+// purgedTopics returns the topics in which a copy has deleted records whose results may not be copied yet.
 func (p *pass) purgedTopics(ctx context.Context, r *reading) map[string]bool {
 	if len(p.lagging) == 0 {
 		return nil
@@ -151,7 +151,7 @@ func (p *pass) purgedTopics(ctx context.Context, r *reading) map[string]bool {
 	var starts []*mirrorv1.Offset
 	for _, t := range r.topics {
 		for i := range t.Partitions {
-			if start := max(r.status(t, i).GetLogStart(), r.status(t, i).GetPurgeOffset()); start > 0 {
+			if start := r.status(t, i).GetLogStart(); start > 0 {
 				starts = append(starts, &mirrorv1.Offset{TopicId: t.ID[:], Partition: int32(i), Offset: start})
 			}
 		}
@@ -177,7 +177,7 @@ func (p *pass) noteAhead() {
 				exemptionTexts[a.exemption] + "; after a failover, an application that writes to it can skip input"})
 		}
 		if a.purged {
-			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "records or tombstones that groups have consumed " +
+			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "records that groups have consumed " +
 				"since their offsets were copied are deleted here; after a failover, the results of those records can be missing"})
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-const purgedNote = "OFFSETS_AHEAD in: records or tombstones that groups have consumed"
+const purgedNote = "OFFSETS_AHEAD in: records that groups have consumed"
 
 // holdOffsets processes a second record, whose result is not copied. The stored offset remains 1.
 func (p *pipeline) holdOffsets() {
@@ -57,19 +57,6 @@ func TestInputThatIsDeletedWhileOffsetsWaitIsNoted(t *testing.T) {
 		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		p.copyOutputUpTo(2)
 		p.want(p.pass(), "")
-	})
-}
-
-func TestTombstonesThatArePurgedWhileOffsetsWaitAreNoted(t *testing.T) {
-	onPipeline(t, func(p *pipeline) {
-		p.holdOffsets()
-		p.purgeInput(2)
-		status := p.status
-		p.status = func(s *mirrorv1.PartitionStatus) {
-			status(s)
-			s.LogStart, s.PurgeOffset = 0, s.GetLogStart()
-		}
-		p.wantNote(p.pass(), purgedNote)
 	})
 }
 

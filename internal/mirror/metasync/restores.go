@@ -76,17 +76,14 @@ func (p *pass) readRestores(ctx context.Context) (states map[string]*adminv1.Res
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	describe := &adminv1.Request_DescribeRestores{DescribeRestores: &adminv1.DescribeRestoresRequest{States: true}}
-	resp, err := client.Call(ctx, p.client, &adminv1.Request{Operation: describe})
+	list := &adminv1.Request_ListRestoredStates{ListRestoredStates: &adminv1.ListRestoredStatesRequest{}}
+	resp, err := client.Call(ctx, p.client, &adminv1.Request{Operation: list})
 	if err != nil {
 		p.log.Debug("cannot list the source's restored topics; retrying", "error", err)
-		return nil, !isOutage(err) && !source.Unreachable(err) // a gateway may reject the request
+		return nil, !isOutage(err) && !source.Unreachable(err) // a gateway or release 0.4.0 rejects the request
 	}
 	states = map[string]*adminv1.RestoredState{}
-	for _, restored := range resp.GetDescribeRestores().GetTopics() { // release 0.4.0 lists only these
-		states[restored.GetTopic()] = &adminv1.RestoredState{RetainUntilMs: restored.GetRetentionResumesMs()}
-	}
-	for _, state := range resp.GetDescribeRestores().GetStates() {
+	for _, state := range resp.GetListRestoredStates().GetStates() {
 		states[state.GetTopic()] = state
 	}
 	return states, true

@@ -54,11 +54,7 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		}
 		if from, found := needed[d.partitionID]; found {
 			d.offset = from
-			if failing || len(p.waits) > 0 {
-				p.keptInput[t.ID] = true
-				p.notes.add(note{kind: kindDeleted, topic: t.Name, message: "the source has deleted records that groups have consumed, " +
-					"and the copy keeps them until the offsets of those groups are copied"})
-			}
+			p.keptInput[t.ID] = failing || len(p.waits) > 0
 		}
 		allowed = append(allowed, d)
 	}
@@ -72,6 +68,16 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		}
 	}
 	return allowed
+}
+
+// noteKeptInput needs neither the source nor the leaders, which forget the source's log start in an election.
+func (p *pass) noteKeptInput() {
+	for _, t := range p.copies() {
+		if t.Mirror.GetRetainUntilMs() == whileInputIsKept {
+			p.notes.add(note{kind: kindDeleted, topic: t.Name, message: "the source has deleted records that groups have consumed, " +
+				"and the copy keeps them until the offsets of those groups are copied"})
+		}
+	}
 }
 
 // followStarts sends the starts to the leaders. The next pass repeats those that do not arrive.

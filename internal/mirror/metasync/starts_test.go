@@ -28,6 +28,7 @@ func TestDeletedInputStaysUntilItsResultsAreCopied(t *testing.T) {
 		p.deferInput(2)
 		p.wantNote(p.passes(), keptNote)
 		p.electController()
+		p.wantNote(p.notes(), keptNote)
 		p.passes()
 		p.want(p.allowedStart, "1")
 		retained := func() bool { return p.image().PausedUntil(p.image().TopicByName("in"), time.Hour) > 0 }

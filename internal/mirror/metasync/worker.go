@@ -226,6 +226,7 @@ func (p *pass) noteStored() {
 	p.noteLateWrites()
 	p.noteDeletedTopics()
 	p.noteAhead()
+	p.noteKeptInput()
 	p.noteGroupLimits()
 	p.noteFindings()
 }

@@ -14,11 +14,12 @@
 package adminv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -102,6 +103,7 @@ type Request struct {
 	//	*Request_KeepBackup
 	//	*Request_ReleaseBackup
 	//	*Request_DeleteClusterBackups
+	//	*Request_ListRestoredStates
 	//	*Request_CreateMirror
 	//	*Request_AlterMirror
 	//	*Request_DeleteMirror
@@ -317,6 +319,15 @@ func (x *Request) GetDeleteClusterBackups() *DeleteClusterBackupsRequest {
 	return nil
 }
 
+func (x *Request) GetListRestoredStates() *ListRestoredStatesRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ListRestoredStates); ok {
+			return x.ListRestoredStates
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetCreateMirror() *CreateMirrorRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_CreateMirror); ok {
@@ -492,6 +503,10 @@ type Request_DeleteClusterBackups struct {
 	DeleteClusterBackups *DeleteClusterBackupsRequest `protobuf:"bytes,82,opt,name=delete_cluster_backups,json=deleteClusterBackups,proto3,oneof"`
 }
 
+type Request_ListRestoredStates struct {
+	ListRestoredStates *ListRestoredStatesRequest `protobuf:"bytes,83,opt,name=list_restored_states,json=listRestoredStates,proto3,oneof"`
+}
+
 type Request_CreateMirror struct {
 	CreateMirror *CreateMirrorRequest `protobuf:"bytes,110,opt,name=create_mirror,json=createMirror,proto3,oneof"`
 }
@@ -572,6 +587,8 @@ func (*Request_ReleaseBackup) isRequest_Operation() {}
 
 func (*Request_DeleteClusterBackups) isRequest_Operation() {}
 
+func (*Request_ListRestoredStates) isRequest_Operation() {}
+
 func (*Request_CreateMirror) isRequest_Operation() {}
 
 func (*Request_AlterMirror) isRequest_Operation() {}
@@ -605,6 +622,7 @@ type Response struct {
 	//	*Response_DescribeTier
 	//	*Response_RestoreTopic
 	//	*Response_DescribeRestores
+	//	*Response_ListRestoredStates
 	//	*Response_AdoptStore
 	//	*Response_ReplaceDisk
 	//	*Response_ListNeededLogs
@@ -707,6 +725,15 @@ func (x *Response) GetDescribeRestores() *DescribeRestoresResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_DescribeRestores); ok {
 			return x.DescribeRestores
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetListRestoredStates() *ListRestoredStatesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ListRestoredStates); ok {
+			return x.ListRestoredStates
 		}
 	}
 	return nil
@@ -867,6 +894,10 @@ type Response_DescribeRestores struct {
 	DescribeRestores *DescribeRestoresResponse `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
 }
 
+type Response_ListRestoredStates struct {
+	ListRestoredStates *ListRestoredStatesResponse `protobuf:"bytes,83,opt,name=list_restored_states,json=listRestoredStates,proto3,oneof"`
+}
+
 type Response_AdoptStore struct {
 	AdoptStore *AdoptStoreResponse `protobuf:"bytes,5,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
@@ -934,6 +965,8 @@ func (*Response_DescribeTier) isResponse_Result() {}
 func (*Response_RestoreTopic) isResponse_Result() {}
 
 func (*Response_DescribeRestores) isResponse_Result() {}
+
+func (*Response_ListRestoredStates) isResponse_Result() {}
 
 func (*Response_AdoptStore) isResponse_Result() {}
 
@@ -2099,7 +2132,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xa2\x12\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\x83\x13\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -2120,7 +2153,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vkeep_backup\x18P \x01(\v2#.chronik.admin.v1.KeepBackupRequestH\x00R\n" +
 	"keepBackup\x12O\n" +
 	"\x0erelease_backup\x18Q \x01(\v2&.chronik.admin.v1.ReleaseBackupRequestH\x00R\rreleaseBackup\x12e\n" +
-	"\x16delete_cluster_backups\x18R \x01(\v2-.chronik.admin.v1.DeleteClusterBackupsRequestH\x00R\x14deleteClusterBackups\x12L\n" +
+	"\x16delete_cluster_backups\x18R \x01(\v2-.chronik.admin.v1.DeleteClusterBackupsRequestH\x00R\x14deleteClusterBackups\x12_\n" +
+	"\x14list_restored_states\x18S \x01(\v2+.chronik.admin.v1.ListRestoredStatesRequestH\x00R\x12listRestoredStates\x12L\n" +
 	"\rcreate_mirror\x18n \x01(\v2%.chronik.admin.v1.CreateMirrorRequestH\x00R\fcreateMirror\x12I\n" +
 	"\falter_mirror\x18o \x01(\v2$.chronik.admin.v1.AlterMirrorRequestH\x00R\valterMirror\x12L\n" +
 	"\rdelete_mirror\x18p \x01(\v2%.chronik.admin.v1.DeleteMirrorRequestH\x00R\fdeleteMirror\x12L\n" +
@@ -2133,7 +2167,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSource\x12I\n" +
 	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
-	"\toperation\"\xf0\f\n" +
+	"\toperation\"\xd2\r\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -2141,7 +2175,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblems\x12M\n" +
 	"\rdescribe_tier\x18\x04 \x01(\v2&.chronik.admin.v1.DescribeTierResponseH\x00R\fdescribeTier\x12M\n" +
 	"\rrestore_topic\x18I \x01(\v2&.chronik.admin.v1.RestoreTopicResponseH\x00R\frestoreTopic\x12Y\n" +
-	"\x11describe_restores\x18J \x01(\v2*.chronik.admin.v1.DescribeRestoresResponseH\x00R\x10describeRestores\x12G\n" +
+	"\x11describe_restores\x18J \x01(\v2*.chronik.admin.v1.DescribeRestoresResponseH\x00R\x10describeRestores\x12`\n" +
+	"\x14list_restored_states\x18S \x01(\v2,.chronik.admin.v1.ListRestoredStatesResponseH\x00R\x12listRestoredStates\x12G\n" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
 	"adoptStore\x12J\n" +
 	"\freplace_disk\x18\x15 \x01(\v2%.chronik.admin.v1.ReplaceDiskResponseH\x00R\vreplaceDisk\x12T\n" +
@@ -2278,68 +2313,73 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
-var file_chronik_admin_v1_admin_proto_goTypes = []any{
-	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
-	(*Request)(nil),                        // 1: chronik.admin.v1.Request
-	(*Response)(nil),                       // 2: chronik.admin.v1.Response
-	(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
-	(*DescribeHiddenRequest)(nil),          // 5: chronik.admin.v1.DescribeHiddenRequest
-	(*DescribeHiddenResponse)(nil),         // 6: chronik.admin.v1.DescribeHiddenResponse
-	(*FinishImportRequest)(nil),            // 7: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),                        // 8: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),            // 9: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil),           // 10: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),                      // 11: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),              // 12: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),             // 13: chronik.admin.v1.AdoptStoreResponse
-	(*ListNeededLogsRequest)(nil),          // 14: chronik.admin.v1.ListNeededLogsRequest
-	(*ListNeededLogsResponse)(nil),         // 15: chronik.admin.v1.ListNeededLogsResponse
-	(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
-	(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
-	nil,                                    // 19: chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
-	(*ListNeededLogsResponse_Replica)(nil), // 20: chronik.admin.v1.ListNeededLogsResponse.Replica
-	nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	nil,                                    // 22: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-	(*ReplaceDiskResponse_Disk)(nil),       // 23: chronik.admin.v1.ReplaceDiskResponse.Disk
-	(*BackupStatusRequest)(nil),            // 24: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 25: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 26: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 27: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 28: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 29: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 30: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 31: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 32: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 33: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 34: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 35: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 36: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 37: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 38: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 39: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 40: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 41: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 42: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 43: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 44: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 45: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 46: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 47: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 48: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 49: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 50: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 51: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 52: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 53: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 54: chronik.admin.v1.ReverseMirrorResponse
-	(*ResyncMirrorResponse)(nil),           // 55: chronik.admin.v1.ResyncMirrorResponse
-	(*InspectSourceResponse)(nil),          // 56: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 57: chronik.admin.v1.ReadSourceResponse
-}
+var (
+	file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_chronik_admin_v1_admin_proto_msgTypes  = make([]protoimpl.MessageInfo, 23)
+	file_chronik_admin_v1_admin_proto_goTypes   = []any{
+		SetDirectoryStateRequest_State(0),      // 0: chronik.admin.v1.SetDirectoryStateRequest.State
+		(*Request)(nil),                        // 1: chronik.admin.v1.Request
+		(*Response)(nil),                       // 2: chronik.admin.v1.Response
+		(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
+		(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
+		(*DescribeHiddenRequest)(nil),          // 5: chronik.admin.v1.DescribeHiddenRequest
+		(*DescribeHiddenResponse)(nil),         // 6: chronik.admin.v1.DescribeHiddenResponse
+		(*FinishImportRequest)(nil),            // 7: chronik.admin.v1.FinishImportRequest
+		(*Problem)(nil),                        // 8: chronik.admin.v1.Problem
+		(*DescribeTierRequest)(nil),            // 9: chronik.admin.v1.DescribeTierRequest
+		(*DescribeTierResponse)(nil),           // 10: chronik.admin.v1.DescribeTierResponse
+		(*TierUsage)(nil),                      // 11: chronik.admin.v1.TierUsage
+		(*AdoptStoreRequest)(nil),              // 12: chronik.admin.v1.AdoptStoreRequest
+		(*AdoptStoreResponse)(nil),             // 13: chronik.admin.v1.AdoptStoreResponse
+		(*ListNeededLogsRequest)(nil),          // 14: chronik.admin.v1.ListNeededLogsRequest
+		(*ListNeededLogsResponse)(nil),         // 15: chronik.admin.v1.ListNeededLogsResponse
+		(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
+		(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
+		(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
+		nil,                                    // 19: chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+		(*ListNeededLogsResponse_Replica)(nil), // 20: chronik.admin.v1.ListNeededLogsResponse.Replica
+		nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+		nil,                                    // 22: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+		(*ReplaceDiskResponse_Disk)(nil),       // 23: chronik.admin.v1.ReplaceDiskResponse.Disk
+		(*BackupStatusRequest)(nil),            // 24: chronik.admin.v1.BackupStatusRequest
+		(*CreateBackupRequest)(nil),            // 25: chronik.admin.v1.CreateBackupRequest
+		(*ListBackupsRequest)(nil),             // 26: chronik.admin.v1.ListBackupsRequest
+		(*DeleteBackupRequest)(nil),            // 27: chronik.admin.v1.DeleteBackupRequest
+		(*RestoreTopicRequest)(nil),            // 28: chronik.admin.v1.RestoreTopicRequest
+		(*DescribeRestoresRequest)(nil),        // 29: chronik.admin.v1.DescribeRestoresRequest
+		(*SkipLostRequest)(nil),                // 30: chronik.admin.v1.SkipLostRequest
+		(*KeepBackupRequest)(nil),              // 31: chronik.admin.v1.KeepBackupRequest
+		(*ReleaseBackupRequest)(nil),           // 32: chronik.admin.v1.ReleaseBackupRequest
+		(*DeleteClusterBackupsRequest)(nil),    // 33: chronik.admin.v1.DeleteClusterBackupsRequest
+		(*ListRestoredStatesRequest)(nil),      // 34: chronik.admin.v1.ListRestoredStatesRequest
+		(*CreateMirrorRequest)(nil),            // 35: chronik.admin.v1.CreateMirrorRequest
+		(*AlterMirrorRequest)(nil),             // 36: chronik.admin.v1.AlterMirrorRequest
+		(*DeleteMirrorRequest)(nil),            // 37: chronik.admin.v1.DeleteMirrorRequest
+		(*ChangeMirrorRequest)(nil),            // 38: chronik.admin.v1.ChangeMirrorRequest
+		(*DescribeMirrorsRequest)(nil),         // 39: chronik.admin.v1.DescribeMirrorsRequest
+		(*DescribeCutoversRequest)(nil),        // 40: chronik.admin.v1.DescribeCutoversRequest
+		(*ReverseMirrorRequest)(nil),           // 41: chronik.admin.v1.ReverseMirrorRequest
+		(*ResyncMirrorRequest)(nil),            // 42: chronik.admin.v1.ResyncMirrorRequest
+		(*InspectSourceRequest)(nil),           // 43: chronik.admin.v1.InspectSourceRequest
+		(*ReadSourceRequest)(nil),              // 44: chronik.admin.v1.ReadSourceRequest
+		(*UndoCutoverRequest)(nil),             // 45: chronik.admin.v1.UndoCutoverRequest
+		(*RestoreTopicResponse)(nil),           // 46: chronik.admin.v1.RestoreTopicResponse
+		(*DescribeRestoresResponse)(nil),       // 47: chronik.admin.v1.DescribeRestoresResponse
+		(*ListRestoredStatesResponse)(nil),     // 48: chronik.admin.v1.ListRestoredStatesResponse
+		(*BackupStatusResponse)(nil),           // 49: chronik.admin.v1.BackupStatusResponse
+		(*CreateBackupResponse)(nil),           // 50: chronik.admin.v1.CreateBackupResponse
+		(*ListBackupsResponse)(nil),            // 51: chronik.admin.v1.ListBackupsResponse
+		(*DeleteClusterBackupsResponse)(nil),   // 52: chronik.admin.v1.DeleteClusterBackupsResponse
+		(*CreateMirrorResponse)(nil),           // 53: chronik.admin.v1.CreateMirrorResponse
+		(*DescribeMirrorsResponse)(nil),        // 54: chronik.admin.v1.DescribeMirrorsResponse
+		(*DescribeCutoversResponse)(nil),       // 55: chronik.admin.v1.DescribeCutoversResponse
+		(*ReverseMirrorResponse)(nil),          // 56: chronik.admin.v1.ReverseMirrorResponse
+		(*ResyncMirrorResponse)(nil),           // 57: chronik.admin.v1.ResyncMirrorResponse
+		(*InspectSourceResponse)(nil),          // 58: chronik.admin.v1.InspectSourceResponse
+		(*ReadSourceResponse)(nil),             // 59: chronik.admin.v1.ReadSourceResponse
+	}
+)
+
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	9,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
@@ -2359,51 +2399,53 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	31, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
 	32, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
 	33, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	34, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	35, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	36, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	37, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	38, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	39, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	40, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	41, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	42, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	43, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	44, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
-	4,  // 29: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	10, // 30: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	45, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	46, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	13, // 33: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	18, // 34: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
-	15, // 35: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
-	6,  // 36: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
-	47, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	48, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	49, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	50, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	51, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	52, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	53, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	54, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	55, // 45: chronik.admin.v1.Response.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorResponse
-	56, // 46: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	57, // 47: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	8,  // 48: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	19, // 49: chronik.admin.v1.ListProblemsResponse.uniform_settings:type_name -> chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
-	11, // 50: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	20, // 51: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
-	21, // 52: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	22, // 53: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-	0,  // 54: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	23, // 55: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
-	3,  // 56: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 57: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	57, // [57:58] is the sub-list for method output_type
-	56, // [56:57] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	34, // 18: chronik.admin.v1.Request.list_restored_states:type_name -> chronik.admin.v1.ListRestoredStatesRequest
+	35, // 19: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	36, // 20: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	37, // 21: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	38, // 22: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	39, // 23: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	40, // 24: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	41, // 25: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	42, // 26: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	43, // 27: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	44, // 28: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	45, // 29: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	4,  // 30: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	10, // 31: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	46, // 32: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	47, // 33: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	48, // 34: chronik.admin.v1.Response.list_restored_states:type_name -> chronik.admin.v1.ListRestoredStatesResponse
+	13, // 35: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	18, // 36: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
+	15, // 37: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
+	6,  // 38: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
+	49, // 39: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	50, // 40: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	51, // 41: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	52, // 42: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	53, // 43: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	54, // 44: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	55, // 45: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	56, // 46: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	57, // 47: chronik.admin.v1.Response.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorResponse
+	58, // 48: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	59, // 49: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	8,  // 50: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	19, // 51: chronik.admin.v1.ListProblemsResponse.uniform_settings:type_name -> chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+	11, // 52: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	20, // 53: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	21, // 54: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	22, // 55: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	0,  // 56: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	23, // 57: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
+	3,  // 58: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 59: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	59, // [59:60] is the sub-list for method output_type
+	58, // [58:59] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2433,6 +2475,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_KeepBackup)(nil),
 		(*Request_ReleaseBackup)(nil),
 		(*Request_DeleteClusterBackups)(nil),
+		(*Request_ListRestoredStates)(nil),
 		(*Request_CreateMirror)(nil),
 		(*Request_AlterMirror)(nil),
 		(*Request_DeleteMirror)(nil),
@@ -2450,6 +2493,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_DescribeTier)(nil),
 		(*Response_RestoreTopic)(nil),
 		(*Response_DescribeRestores)(nil),
+		(*Response_ListRestoredStates)(nil),
 		(*Response_AdoptStore)(nil),
 		(*Response_ReplaceDisk)(nil),
 		(*Response_ListNeededLogs)(nil),

@@ -249,9 +249,7 @@ func (x *RestoreTopicResponse) GetShareOffsets() []*RestoreTopicResponse_Offset 
 
 // DescribeRestoresRequest requests the topics that are being restored or copied, or whose retention is still paused.
 type DescribeRestoresRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Also lists what a mirror copies.
-	States        bool `protobuf:"varint,30,opt,name=states,proto3" json:"states,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,18 +284,10 @@ func (*DescribeRestoresRequest) Descriptor() ([]byte, []int) {
 	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *DescribeRestoresRequest) GetStates() bool {
-	if x != nil {
-		return x.States
-	}
-	return false
-}
-
 type DescribeRestoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name, without the topics on which the client lacks DESCRIBE.
-	Topics        []*TopicRestore  `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	States        []*RestoredState `protobuf:"bytes,30,rep,name=states,proto3" json:"states,omitempty"`
+	Topics        []*TopicRestore `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,7 +329,82 @@ func (x *DescribeRestoresResponse) GetTopics() []*TopicRestore {
 	return nil
 }
 
-func (x *DescribeRestoresResponse) GetStates() []*RestoredState {
+// ListRestoredStatesRequest is sent by mirrors, whose user may have no permission on the cluster.
+type ListRestoredStatesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRestoredStatesRequest) Reset() {
+	*x = ListRestoredStatesRequest{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRestoredStatesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRestoredStatesRequest) ProtoMessage() {}
+
+func (x *ListRestoredStatesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRestoredStatesRequest.ProtoReflect.Descriptor instead.
+func (*ListRestoredStatesRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{4}
+}
+
+type ListRestoredStatesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without the topics on which the client lacks DESCRIBE.
+	States        []*RestoredState `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRestoredStatesResponse) Reset() {
+	*x = ListRestoredStatesResponse{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRestoredStatesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRestoredStatesResponse) ProtoMessage() {}
+
+func (x *ListRestoredStatesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRestoredStatesResponse.ProtoReflect.Descriptor instead.
+func (*ListRestoredStatesResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListRestoredStatesResponse) GetStates() []*RestoredState {
 	if x != nil {
 		return x.States
 	}
@@ -361,7 +426,7 @@ type RestoredState struct {
 
 func (x *RestoredState) Reset() {
 	*x = RestoredState{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +438,7 @@ func (x *RestoredState) String() string {
 func (*RestoredState) ProtoMessage() {}
 
 func (x *RestoredState) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +451,7 @@ func (x *RestoredState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredState.ProtoReflect.Descriptor instead.
 func (*RestoredState) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RestoredState) GetTopic() string {
@@ -440,7 +505,7 @@ type TopicRestore struct {
 
 func (x *TopicRestore) Reset() {
 	*x = TopicRestore{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +517,7 @@ func (x *TopicRestore) String() string {
 func (*TopicRestore) ProtoMessage() {}
 
 func (x *TopicRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +530,7 @@ func (x *TopicRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRestore.ProtoReflect.Descriptor instead.
 func (*TopicRestore) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{5}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TopicRestore) GetTopic() string {
@@ -566,7 +631,7 @@ type PartitionRestore struct {
 
 func (x *PartitionRestore) Reset() {
 	*x = PartitionRestore{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +643,7 @@ func (x *PartitionRestore) String() string {
 func (*PartitionRestore) ProtoMessage() {}
 
 func (x *PartitionRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +656,7 @@ func (x *PartitionRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionRestore.ProtoReflect.Descriptor instead.
 func (*PartitionRestore) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{6}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PartitionRestore) GetPartition() int32 {
@@ -665,7 +730,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +742,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +755,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LostRange) GetTopic() string {
@@ -732,7 +797,7 @@ type SkipLostRequest struct {
 
 func (x *SkipLostRequest) Reset() {
 	*x = SkipLostRequest{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +809,7 @@ func (x *SkipLostRequest) String() string {
 func (*SkipLostRequest) ProtoMessage() {}
 
 func (x *SkipLostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +822,7 @@ func (x *SkipLostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipLostRequest.ProtoReflect.Descriptor instead.
 func (*SkipLostRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{8}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SkipLostRequest) GetPartitions() []*SkipLostRequest_Partition {
@@ -781,7 +846,7 @@ type RestoreTopicResponse_Offset struct {
 
 func (x *RestoreTopicResponse_Offset) Reset() {
 	*x = RestoreTopicResponse_Offset{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +858,7 @@ func (x *RestoreTopicResponse_Offset) String() string {
 func (*RestoreTopicResponse_Offset) ProtoMessage() {}
 
 func (x *RestoreTopicResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +920,7 @@ type SkipLostRequest_Partition struct {
 
 func (x *SkipLostRequest_Partition) Reset() {
 	*x = SkipLostRequest_Partition{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +932,7 @@ func (x *SkipLostRequest_Partition) String() string {
 func (*SkipLostRequest_Partition) ProtoMessage() {}
 
 func (x *SkipLostRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +945,7 @@ func (x *SkipLostRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipLostRequest_Partition.ProtoReflect.Descriptor instead.
 func (*SkipLostRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{8, 0}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *SkipLostRequest_Partition) GetTopicId() []byte {
@@ -934,12 +999,13 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x04 \x01(\x11R\vleaderEpoch\x12\x1a\n" +
-	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"1\n" +
-	"\x17DescribeRestoresRequest\x12\x16\n" +
-	"\x06states\x18\x1e \x01(\bR\x06states\"\x8b\x01\n" +
+	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"\x19\n" +
+	"\x17DescribeRestoresRequest\"R\n" +
 	"\x18DescribeRestoresResponse\x126\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\x127\n" +
-	"\x06states\x18\x1e \x03(\v2\x1f.chronik.admin.v1.RestoredStateR\x06states\"\xa7\x01\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\"\x1b\n" +
+	"\x19ListRestoredStatesRequest\"U\n" +
+	"\x1aListRestoredStatesResponse\x127\n" +
+	"\x06states\x18\x01 \x03(\v2\x1f.chronik.admin.v1.RestoredStateR\x06states\"\xa7\x01\n" +
 	"\rRestoredState\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12=\n" +
@@ -997,35 +1063,37 @@ func file_chronik_admin_v1_restore_proto_rawDescGZIP() []byte {
 }
 
 var (
-	file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+	file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 	file_chronik_admin_v1_restore_proto_goTypes  = []any{
 		(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
 		(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
 		(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
 		(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
-		(*RestoredState)(nil),               // 4: chronik.admin.v1.RestoredState
-		(*TopicRestore)(nil),                // 5: chronik.admin.v1.TopicRestore
-		(*PartitionRestore)(nil),            // 6: chronik.admin.v1.PartitionRestore
-		(*LostRange)(nil),                   // 7: chronik.admin.v1.LostRange
-		(*SkipLostRequest)(nil),             // 8: chronik.admin.v1.SkipLostRequest
-		(*RestoreTopicResponse_Offset)(nil), // 9: chronik.admin.v1.RestoreTopicResponse.Offset
-		(*SkipLostRequest_Partition)(nil),   // 10: chronik.admin.v1.SkipLostRequest.Partition
-		(*v1.MirrorBarrier)(nil),            // 11: chronik.cluster.v1.MirrorBarrier
+		(*ListRestoredStatesRequest)(nil),   // 4: chronik.admin.v1.ListRestoredStatesRequest
+		(*ListRestoredStatesResponse)(nil),  // 5: chronik.admin.v1.ListRestoredStatesResponse
+		(*RestoredState)(nil),               // 6: chronik.admin.v1.RestoredState
+		(*TopicRestore)(nil),                // 7: chronik.admin.v1.TopicRestore
+		(*PartitionRestore)(nil),            // 8: chronik.admin.v1.PartitionRestore
+		(*LostRange)(nil),                   // 9: chronik.admin.v1.LostRange
+		(*SkipLostRequest)(nil),             // 10: chronik.admin.v1.SkipLostRequest
+		(*RestoreTopicResponse_Offset)(nil), // 11: chronik.admin.v1.RestoreTopicResponse.Offset
+		(*SkipLostRequest_Partition)(nil),   // 12: chronik.admin.v1.SkipLostRequest.Partition
+		(*v1.MirrorBarrier)(nil),            // 13: chronik.cluster.v1.MirrorBarrier
 	}
 )
 
 var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
-	5,  // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
-	9,  // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
-	9,  // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
-	5,  // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
-	4,  // 4: chronik.admin.v1.DescribeRestoresResponse.states:type_name -> chronik.admin.v1.RestoredState
-	11, // 5: chronik.admin.v1.RestoredState.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
-	6,  // 6: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
-	6,  // 7: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
-	7,  // 8: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
-	10, // 9: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
-	7,  // 10: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
+	7,  // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
+	11, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	11, // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	7,  // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
+	6,  // 4: chronik.admin.v1.ListRestoredStatesResponse.states:type_name -> chronik.admin.v1.RestoredState
+	13, // 5: chronik.admin.v1.RestoredState.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
+	8,  // 6: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
+	8,  // 7: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
+	9,  // 8: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
+	12, // 9: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
+	9,  // 10: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
 	11, // [11:11] is the sub-list for method output_type
 	11, // [11:11] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
@@ -1044,7 +1112,7 @@ func file_chronik_admin_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_restore_proto_rawDesc), len(file_chronik_admin_v1_restore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

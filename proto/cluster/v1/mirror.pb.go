@@ -707,7 +707,7 @@ func (x *MirrorCutover) GetPartitions() []*MirrorCutover_Partition {
 type MirrorOffsetsAhead struct {
 	state     protoimpl.MessageState       `protogen:"open.v1"`
 	Exemption MirrorOffsetsAhead_Exemption `protobuf:"varint,1,opt,name=exemption,proto3,enum=chronik.cluster.v1.MirrorOffsetsAhead_Exemption" json:"exemption,omitempty"`
-	// The copy has deleted records or tombstones that groups have consumed, but whose results may not be copied.
+	// The copy has deleted records that groups have consumed, but whose results may not be copied.
 	Purged        bool `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
