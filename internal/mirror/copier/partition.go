@@ -267,6 +267,7 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	if err := p.checkStoredLocked(); err != nil {
 		s.StoreError = metadata.Clip(err.Error())
 	}
+	s.NoRoom = p.copy.Directory().CopyRoom() <= 0
 	if p.start.source > log.Start {
 		s.DeferredStart = p.start.source
 	}

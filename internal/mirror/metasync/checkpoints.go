@@ -50,7 +50,7 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading, deferred []de
 	if noOffsets && !p.anyAhead() {
 		p.held = nil
 		p.findUncopiedGroups(r, nil)
-		p.followStarts(ctx, deferred)
+		p.followStarts(ctx, p.allowedStarts(ctx, r, deferred, nil))
 		return
 	}
 	current := &checkpoint{groups: r.groups, truncations: p.truncations(), ends: p.readAllEnds(ctx, r), deferred: deferred}

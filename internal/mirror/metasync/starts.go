@@ -46,15 +46,16 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 	}
 	needed, img := p.neededInput(ctx, r, starts), p.img.Load()
 	p.keptInput = map[metadata.ID]bool{}
+	full := r.fullNodes()
 	failing := len(r.groups.errs)+len(p.storeErrors) > 0
 	for _, d := range deferred {
 		t := img.TopicByID(d.topic)
 		if t == nil {
 			continue
 		}
-		if from, found := needed[d.partitionID]; found {
+		if from, found := needed[d.partitionID]; found && !occupies(t, d.index, full) {
 			d.offset = from
-			p.keptInput[t.ID] = failing || len(p.waits) > 0
+			p.keptInput[t.ID] = failing || len(p.waits) > 0 || r.groups.topicErrs[t.Name] != nil
 		}
 		allowed = append(allowed, d)
 	}
@@ -68,6 +69,23 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		}
 	}
 	return allowed
+}
+
+// fullNodes returns the leaders that lack disk space. Kept input on such a node could keep its results from ever being copied.
+func (r *reading) fullNodes() map[int32]bool {
+	full := map[int32]bool{}
+	for _, t := range r.topics {
+		for i, partition := range t.Partitions {
+			if r.status(t, i).GetNoRoom() {
+				full[partition.Leader] = true
+			}
+		}
+	}
+	return full
+}
+
+func occupies(t *metadata.Topic, index int32, nodes map[int32]bool) bool {
+	return int(index) < len(t.Partitions) && slices.ContainsFunc(t.Partitions[index].Replicas, func(id int32) bool { return nodes[id] })
 }
 
 // noteKeptInput needs neither the source nor the leaders, which forget the source's log start in an election.
@@ -126,27 +144,47 @@ func (p *pass) neededInput(ctx context.Context, r *reading, starts []*mirrorv1.O
 		asked[partitionOf(start)] = true
 	}
 	stored := map[string]*mirrorv1.ListResponse_Group{}
-	var unread []*mirrorv1.ListResponse_Group
+	var unread, following []*mirrorv1.ListResponse_Group
 	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, starts...) {
 		stored[string(g.GetId())] = g
-		read := r.groups.byID[string(g.GetId())]
-		if len(r.groups.errs) > 0 && !g.GetMoved() && (read == nil || !read.read || read.failed) {
+		if g.GetMoved() {
+			continue
+		}
+		following = append(following, g)
+		if read := r.groups.byID[string(g.GetId())]; len(r.groups.errs) > 0 && (read == nil || !read.read || read.failed) {
 			unread = append(unread, g)
 		}
 	}
 	needs.addUnread(unread, asked)
+	needs.addUnread(following, r.inUnreadTopics(asked))
 	for id, g := range r.groups.byID {
 		needs.addGroup(r.groups.topics, g, stored[id], asked)
 	}
 	return needs
 }
 
-// addUnread adds everything above the stored offsets of groups whose offsets at the source are unknown.
+// inUnreadTopics returns the partitions in whose topics the source has failed for some group, as during an outage of a share coordinator.
+func (r *reading) inUnreadTopics(partitions map[partitionID]bool) map[partitionID]bool {
+	unread := map[partitionID]bool{}
+	for name := range r.groups.topicErrs {
+		t := r.groups.topics[name]
+		for i := range t.Partitions {
+			if at := (partitionID{t.ID, int32(i)}); partitions[at] {
+				unread[at] = true
+			}
+		}
+	}
+	return unread
+}
+
+// addUnread adds everything above the stored offsets of groups, in partitions where their offsets at the source are unknown.
 func (n inputNeeds) addUnread(groups []*mirrorv1.ListResponse_Group, asked map[partitionID]bool) {
 	partial, covering := map[metadata.ID]int{}, map[partitionID]int{} // numbers of groups
 	for _, g := range groups {
 		for _, o := range g.GetExpired() {
-			n.add(partitionOf(o), o.GetOffset())
+			if at := partitionOf(o); asked[at] {
+				n.add(at, o.GetOffset())
+			}
 		}
 		for _, t := range g.GetPartial() {
 			id := metadata.ID(t.GetTopicId())

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -51,6 +54,10 @@ func TestWhichGroupsKeepDeletedInput(t *testing.T) {
 			p.commit("g", "in", 5)
 			p.groups[0] = &mirrorv1.ListResponse_Group{Id: []byte("g"), Moved: true}
 		}, "5"},
+		"a group whose results wait for disk space": {func(p *pipeline) {
+			p.process()
+			p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable, s.NoRoom = 1, 1, true }
+		}, "5"},
 		"an unreadable group": {(*pipeline).loseCoordinator, "1"},
 		"an unreadable group with an offset in another partition": {func(p *pipeline) {
 			p.loseCoordinator()
@@ -94,6 +101,23 @@ func TestAnOlderCheckpointDoesNotCoverALaterDeletion(t *testing.T) {
 		p.copyOutputUpTo(2)
 		p.pass()
 		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+		p.want(p.allowedStart, "1")
+	})
+}
+
+func TestDeletedInputStaysWhileTheOffsetsInItsTopicAreUnreadable(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.deferInput(5)
+		on(p.rig, func(req *kmsg.OffsetFetchRequest) kmsg.Response {
+			failed := kmsg.OffsetFetchResponseGroupTopic{Topic: "in", TopicID: p.image().TopicByName("in").ID}
+			failed.Partitions = []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: -1, ErrorCode: kerr.UnknownServerError.Code}}
+			return &kmsg.OffsetFetchResponse{Version: req.Version, Groups: []kmsg.OffsetFetchResponseGroup{
+				{Group: "g", Topics: []kmsg.OffsetFetchResponseGroupTopic{failed}},
+			}}
+		})
+		notes := p.passes()
+		p.wantNote(notes, "ERROR in: cannot read the offsets")
+		p.wantNote(notes, keptNote)
 		p.want(p.allowedStart, "1")
 	})
 }

@@ -905,6 +905,8 @@ type PartitionStatus struct {
 	Unreadable string `protobuf:"bytes,61,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// The source's log start offset, if the copy keeps the records below it until FollowStarts. Otherwise 0.
 	DeferredStart int64 `protobuf:"varint,62,opt,name=deferred_start,json=deferredStart,proto3" json:"deferred_start,omitempty"`
+	// The leader's disk admits no further copied records.
+	NoRoom        bool `protobuf:"varint,63,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1044,13 @@ func (x *PartitionStatus) GetDeferredStart() int64 {
 		return x.DeferredStart
 	}
 	return 0
+}
+
+func (x *PartitionStatus) GetNoRoom() bool {
+	if x != nil {
+		return x.NoRoom
+	}
+	return false
 }
 
 // SyncStatus is the result of copying a mirror's metadata.
@@ -1443,7 +1452,7 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"STATE_NONE\x10\x02\x12\r\n" +
 	"\tSTATE_OFF\x10\x03\x12\x10\n" +
 	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
-	"\x0eSTATE_CUT_OVER\x10\x05\"\xe0\x03\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\xf9\x03\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -1467,7 +1476,8 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18= \x01(\tR\n" +
 	"unreadable\x12%\n" +
-	"\x0edeferred_start\x18> \x01(\x03R\rdeferredStart\"\xa6\x04\n" +
+	"\x0edeferred_start\x18> \x01(\x03R\rdeferredStart\x12\x17\n" +
+	"\ano_room\x18? \x01(\bR\x06noRoom\"\xa6\x04\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +

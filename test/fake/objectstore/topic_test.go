@@ -483,9 +483,23 @@ func TestPermissionsOfATopicRestore(t *testing.T) {
 		if topics, err := c.describeRestores(bob); err != nil || len(topics) != 0 {
 			t.Errorf("describe without DESCRIBE on the topic: %v, %v", topics, err)
 		}
+		countStates := func() int {
+			list := &adminv1.Request_ListRestoredStates{ListRestoredStates: &adminv1.ListRestoredStatesRequest{}}
+			resp, err := client.Call(c.Ctx, bob, &adminv1.Request{Operation: list})
+			testcluster.Must(t, err)
+			return len(resp.GetListRestoredStates().GetStates())
+		}
+		if n := countStates(); n != 0 {
+			t.Errorf("%d states are listed without DESCRIBE on the topic", n)
+		}
 		grant(permission(kadm.NewACLs().Topics("new"), kadm.OpDescribe))
 		if topics, err := c.describeRestores(bob); err != nil || len(topics) != 1 {
 			t.Errorf("describe with DESCRIBE on the topic: %v, %v", topics, err)
+		}
+		_, err = c.Admin.DeleteACLs(c.Ctx, needed[0].acl)
+		testcluster.Must(t, err)
+		if n := countStates(); n != 1 {
+			t.Errorf("%d states are listed with DESCRIBE only on the topic", n)
 		}
 	})
 }
