@@ -113,6 +113,33 @@ func TestGosSerializerKeepsTheIDOfAKeyAndOfAnImport(t *testing.T) {
 	}
 }
 
+func TestGosSerializerFindsTheFileOfAKeyWithANewImport(t *testing.T) {
+	sent := strings.Replace(printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), "message Order", "import \"d.proto\";\n\nmessage Order", 1)
+	uses := func(version string) string {
+		return typeProtobuf + `,"references":[{"name":"d.proto","subject":"d.proto","version":` + version + `}]`
+	}
+	script(t,
+		register("d.proto", `message D {}`, typeProtobuf), `{"id":1}`,
+		register("a-key", sent, uses("1")), `{"id":2}`,
+		register("d.proto", `message D { optional int32 a = 1; }`, typeProtobuf), `{"id":3}`,
+		register("a-key", sent+"// the file", uses("2")), `{"id":4}`,
+		register("a-key", sent, uses("2")), `{"id":4}`,
+		register("a-key", sent, uses("1")), `{"id":2}`,
+	)
+}
+
+func TestAProducerDoesNotReturnToTheCopiedVersionThatItHasSuperseded(t *testing.T) {
+	sent := body(descriptorOf(t, orderSource), typeProtobuf)
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("shop.Order.Paid", orderSource, typeProtobuf, `"id":1,"copied":true`), `{}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		"POST /subjects/shop.Order.Paid/versions?normalize=true "+sent, `{"version":2}`,
+		"POST /subjects/shop.Order.Paid/versions?normalize=true "+sent, `{"version":2}`,
+		"POST /subjects/shop.Order.Paid?normalize=true "+sent, `{"version":2}`,
+	)
+}
+
 func TestImportedProtobufIDsKeepTheirIndexes(t *testing.T) {
 	script(t,
 		`PUT /mode {"mode":"IMPORT"}`, `{}`,

@@ -79,18 +79,18 @@ func (g *Guard) checkWithheld(t *metadata.Topic, id int32, source string) error 
 		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in the mirrored cluster %s, whose records would then decode wrongly here; "+
 			"delete topic %s if no record uses its IDs, or %s if none uses that cluster's.", id, source, t.Name, remedy)
 	}
-	img, excluded := g.image.Load(), false
+	img, withoutSchemas := g.image.Load(), map[string]bool{}
 	for _, m := range img.Mirrors() {
 		switch {
 		case m.GetSourceClusterId() != source:
 		case !g.o.Selects(m):
-			excluded = true
+			withoutSchemas[m.GetName()] = true
 		case !img.MirrorIsComplete(m): // without the guard, it would copy the ID
 			return reject(fmt.Sprintf("add %s to the excluded topics of mirror %s", metadata.SchemaRegistryTopic, m.GetName()))
 		}
 	}
 	for copied := range img.Topics() {
-		if !excluded && copied.Mirror.GetSourceClusterId() == source {
+		if copied.Mirror.GetSourceClusterId() == source && !withoutSchemas[copied.Mirror.GetMirror()] {
 			return reject("set registry.external.topic=")
 		}
 	}

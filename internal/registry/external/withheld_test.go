@@ -26,7 +26,10 @@ func TestAnIDIsWithheldWhileMirroredRecordsMayNeedIt(t *testing.T) {
 		"a running mirror":          {mirror(), "add __schema_registry to the excluded topics of mirror m"},
 		"a mirror without schemas":  {mirror(metadata.SchemaRegistryTopic), "<nil>"},
 		"the topic of a former one": {topic, "set registry.external.topic="},
-		"nothing of the source":     {nil, "<nil>"},
+		"another mirror without schemas": {append([]*metadata.Record{
+			metadata.MirrorRecord(&clusterv1.Mirror{Name: "other", SourceClusterId: "source", ExcludeTopics: []string{metadata.SchemaRegistryTopic}}),
+		}, topic...), "set registry.external.topic="},
+		"nothing of the source": {nil, "<nil>"},
 	} {
 		g := New(Options{Selects: func(m *clusterv1.Mirror) bool { return len(m.GetExcludeTopics()) == 0 }})
 		img, _ := metadata.Empty().Apply(1, c.records)

@@ -98,10 +98,10 @@ func (s *State) keepCopiedID(ctx context.Context, sub *Submission, sent, complet
 		return found, nil
 	}
 	v, err := s.findRegistered(ctx, &earlier, sent, completed, false)
-	if err != nil {
-		return nil, err
+	if v == nil || s.servesPoorly(sent, v) { // the producer has then superseded it
+		return found, err
 	}
-	return cmp.Or(v, found), nil
+	return v, err
 }
 
 // preferCopiedKey reconsiders the version that a key has found in its subject. Confluent has separate IDs for the spellings of a

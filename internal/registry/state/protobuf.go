@@ -88,7 +88,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		}
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
-			c.search.findOrder(sub.Subject, c.normalized)
+			c.search.findOrder(sub.Subject, c.References, c.normalized)
 		}
 		switch {
 		case !parsed.Ambiguous() || sub.FirstLevel:
@@ -112,14 +112,14 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 }
 
 // findOrder sets ordered and contested. References do not affect the indexes.
-func (p *protobufSearch) findOrder(subject string, normalized bool) {
+func (p *protobufSearch) findOrder(subject string, references []Reference, normalized bool) {
 	for _, v := range p.state.Versions(subject, Live) {
 		stored := p.state.SchemaOf(v)
 		if stored.Type != schema.Protobuf {
 			continue
 		}
 		fit := p.compare(stored, normalized)
-		if fit == protobuf.Guarded && p.ordered == nil && (p.forKey || p.forImport) {
+		if fit == protobuf.Guarded && p.ordered == nil && (p.forKey || p.forImport) && slices.Equal(references, stored.References) {
 			p.contested = true // a later version must not replace the ID of a key, or of a file that a key imports
 			return
 		}
@@ -263,14 +263,17 @@ func withLoose(candidates []*candidate) []*candidate {
 // supersedes reports whether a candidate deserves a new version although v has its declarations, because not all readers of v
 // resolve its indexes. It never does for an earlier version, which would become the latest.
 func (s *State) supersedes(c *candidate, v *Version) bool {
+	return v == last(s.Versions(v.Subject, Live)) && s.servesPoorly(c, v)
+}
+
+func (s *State) servesPoorly(c *candidate, v *Version) bool {
 	if c.search == nil || c.parsed.Protobuf().Ambiguous() || c.search.writer.HidesOrder() {
 		return false
 	}
 	if c.search.forKey || c.search.forImport && c.normalized {
 		return false // a new ID would move each key to another partition, also if the key's file imports this one
 	}
-	isLatest := v == last(s.Versions(v.Subject, Live))
-	return isLatest && c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
+	return c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
 }
 
 func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
