@@ -89,6 +89,9 @@ func (n *Node) buildRegistry() {
 	var api *registry.API
 	n.registry.schemas = registry.NewSchemas(o, registry.SchemaOptions{
 		MaxBytes: c.RegistryMaxBytes, MemoryLimit: c.MemoryLimit, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
+		Writable: func(current *state.State, subject string) error {
+			return n.registry.follower.Writable(current, subject)
+		},
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},

@@ -33,6 +33,8 @@ type SchemaOptions struct {
 	Listens     bool         // the node has registry.listeners
 	Controller  binding.Controller
 	Peers       rpc.Conn
+	// Writable is APIOptions.Writable.
+	Writable func(state *state.State, subject string) error
 	// Serve handles an API request on the leader, with Read and Update.
 	Serve func(context.Context, *registryv1.Request) (*registryv1.Response, error)
 }
@@ -159,21 +161,15 @@ func (s *Schemas) Problems() []problem.Problem {
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
 	default:
-		return append(s.sizeWarnings(p.state.Usage().Bytes), importWarnings(p.state, s.Image())...)
+		return append(s.sizeWarnings(p.state.Usage().Bytes), importWarnings(p.state, s.settings.Writable)...)
 	}
 }
 
 // importWarnings reports what an interrupted copy leaves, which producers would notice only with their next schema. A mirrored
 // subject has the mode of its source until the cutover.
-func importWarnings(current *state.State, img *metadata.Image) []problem.Problem {
-	mirrored := map[string]bool{}
-	for _, m := range img.Mirrors() {
-		if !img.MirrorIsComplete(m) {
-			mirrored[m.GetSourceClusterId()] = true
-		}
-	}
+func importWarnings(current *state.State, writable func(*state.State, string) error) []problem.Problem {
 	importing := slices.DeleteFunc(current.SubjectsWithMode(), func(subject string) bool {
-		return subject == state.Global || current.Mode(subject) != state.Import || mirrored[current.CopiedFrom(subject)]
+		return subject == state.Global || current.Mode(subject) != state.Import || writable(current, subject) != nil
 	})
 	if len(importing) == 0 {
 		return nil

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 )
 
@@ -46,7 +45,10 @@ func TestSubjectsInTheModeImportAreReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := importWarnings(current, metadata.Empty()); len(got) != c.want {
+		if got := importWarnings(current, func(*state.State, string) error { return state.ErrNotFound }); len(got) > 0 {
+			t.Errorf("%+v: the warnings of a mirrored subject are %v", c, got)
+		}
+		if got := importWarnings(current, func(*state.State, string) error { return nil }); len(got) != c.want {
 			t.Errorf("%+v: the warnings are %v", c, got)
 		}
 	}

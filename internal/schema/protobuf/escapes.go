@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -13,9 +12,8 @@ var (
 	escapeSequence   = regexp.MustCompile(`(?s)\\(?:[xX][[:xdigit:]]{1,2}|[0-7]{1,3}|.)`)
 	indentedControl  = regexp.MustCompile(`[\x00-\x1f] *`)
 	// codePoint is what Karapace leaves of a Unicode escape.
-	codePoint  = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
-	codePoints = regexp.MustCompile(`(?:` + codePoint.String() + `)+`)
-	highBytes  = regexp.MustCompile(`[\x80-\xff]+`)
+	codePoint = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
+	highBytes = regexp.MustCompile(`[\x80-\xff]+`)
 	// quoting removes what printers spell differently.
 	quoting = strings.NewReplacer(`"`, "", `\`, "", "\x7f", "")
 )
@@ -34,7 +32,7 @@ func WithoutEscapes(text string) string {
 		for range maxPrints {
 			content = escapeSequence.ReplaceAllStringFunc(content, resolveEscape)
 		}
-		content = codePoints.ReplaceAllStringFunc(content, resolveCodePoints)
+		content = codePoint.ReplaceAllStringFunc(content, resolveCodePoint)
 		content = highBytes.ReplaceAllStringFunc(content, decodeUTF8)
 		return `"` + quoting.Replace(indentedControl.ReplaceAllString(content, "")) + `"`
 	})
@@ -56,18 +54,10 @@ func resolveEscape(sequence string) string {
 	return rest
 }
 
-// resolveCodePoints takes consecutive escapes, because two can form a surrogate pair.
-func resolveCodePoints(sequences string) string {
-	var units []uint16
-	for _, sequence := range codePoint.FindAllString(sequences, -1) {
-		code, _ := strconv.ParseInt(sequence[1:], 16, 32) // a value out of range becomes the replacement character
-		if utf16.IsSurrogate(rune(code)) {
-			units = append(units, uint16(code))
-		} else {
-			units = utf16.AppendRune(units, rune(code))
-		}
-	}
-	return string(utf16.Decode(units))
+// resolveCodePoint returns the replacement character for a surrogate and for a value out of range, as the parser does.
+func resolveCodePoint(sequence string) string {
+	code, _ := strconv.ParseInt(sequence[1:], 16, 32)
+	return string(rune(code))
 }
 
 // decodeUTF8 joins the characters that stand for the bytes of another, as they do after escapes of single bytes.
