@@ -33,6 +33,7 @@ func (d *decision) syncMirrorTopic(c *clusterv1.SyncMirrorTopic) (*clusterv1.Ans
 		err = d.replaceMirrorTopic(m, t, c)
 	case c.GetRevive():
 		err = d.reviveMirrorTopic(m, from)
+	case t == nil && (from.RetainUntilMs != nil || len(from.GetBarriers()) > 0): // such a command lacks the properties
 	case t == nil && (m.GetClosed() || d.img.DeletedAfterCutover(m.GetName(), from.GetName(), from.GetSourceTopicId())):
 	case t == nil:
 		err = d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)

@@ -19,11 +19,24 @@ func (i *Image) MirrorFindings(mirror string) *clusterv1.MirrorFindings {
 	return i.findings[mirror].message
 }
 
-// OffsetsHeld reports whether a topic is a copy whose mirror holds the offsets of groups back.
-func (i *Image) OffsetsHeld(topic ID) bool {
+// OffsetsHeld reports whether a topic is a copy whose mirror holds the offsets of groups back, or has a copy that they wait for
+// and that was last complete before a time. The findings omit that while a copy catches up, or while the controller lacks the source.
+func (i *Image) OffsetsHeld(topic ID, beforeMillis int64) bool {
 	t := i.TopicByID(topic)
 	if t == nil || !t.Mirroring() {
 		return false
+	}
+	if len(i.Mirror(t.Mirror.GetMirror()).GetGroups()) == 0 {
+		return false
+	}
+	lags := func(p *Partition) bool {
+		synced := p.Mirror().GetProgress().GetSyncedMs()
+		return synced > 0 && synced < beforeMillis
+	}
+	for other := range i.MirrorTopics(t.Mirror.GetMirror()) {
+		if other.Mirroring() && other.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_STOPPED && slices.ContainsFunc(other.Partitions, lags) {
+			return true
+		}
 	}
 	return slices.ContainsFunc(i.MirrorFindings(t.Mirror.GetMirror()).GetNotes(), func(n *clusterv1.MirrorFindings_Note) bool {
 		return n.GetCheck() == clusterv1.MirrorFindings_CHECK_OFFSETS

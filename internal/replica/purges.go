@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -170,14 +171,15 @@ func (p *Partition) purgeLimit() int64 {
 // offsetsAreOutdated reports whether groups may have consumed the tombstones of a copy at the source, without their offsets showing
 // that here. During a pause or an outage, the tombstones would otherwise expire before the failover.
 func (p *Partition) offsetsAreOutdated() bool {
-	const shortestPatienceMillis = 5000
+	const shortestPatienceMillis, storedProgressMillis = 5000, 45_000 // other leaders store their progress at other times
 	img := p.manager.img.Load()
 	state := img.Partition(p.TopicID, p.Index)
 	if state == nil || state.Mirror().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_COPYING {
 		return false
 	}
 	synced, patience := state.Mirror().GetProgress().GetSyncedMs(), max(p.Config().DeleteRetentionMillis/2, shortestPatienceMillis)
-	return img.OffsetsHeld(p.TopicID) || synced > 0 && time.Now().UnixMilli()-synced > patience
+	now := clock.Wall{}.NowMillis()
+	return synced > 0 && now-synced > patience || img.OffsetsHeld(p.TopicID, now-max(patience, storedProgressMillis))
 }
 
 type purgeLease struct {

@@ -211,7 +211,7 @@ func revivedRecords(m mirrors.Mirror) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("these records are deleted at the source, but stay readable here, because groups may have to process them again: %s; "+
-		"their retention can still apply, so process them soon; if they were erased on purpose, repeat that with 'chronik-server topic truncate'", strings.Join(partitions, ", "))}
+		"retention can delete them, so process them soon; if they were erased on purpose, repeat that with 'chronik-server topic truncate'", strings.Join(partitions, ", "))}
 }
 
 // stopCauses returns a line for each cause of stopped topics. A failover erases the cause, and the last known lag is from before it.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -28,7 +29,11 @@ type deferredStart struct {
 // readDeferredStarts must precede the reading of the groups, because only later offsets show who has consumed the deleted records.
 func (p *pass) readDeferredStarts(ctx context.Context, topics []*metadata.Topic) (deferred []deferredStart) {
 	local, _ := p.readLocal(ctx)
+	p.keptInput = map[metadata.ID]bool{}
 	for _, t := range topics {
+		// A new leader knows the source's log start only after its first fetch.
+		unknown := slices.ContainsFunc(local[t.ID], func(s *mirrorv1.PartitionStatus) bool { return !mirror.Verified(s) })
+		p.keptInput[t.ID] = unknown && t.Mirror.GetRetainUntilMs() == whileInputIsKept
 		for _, s := range local[t.ID] {
 			if s.GetDeferredStart() > 0 {
 				deferred = append(deferred, deferredStart{partitionID{t.ID, s.GetIndex()}, s.GetLeaderEpoch(), s.GetDeferredStart()})
@@ -45,7 +50,6 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		starts = append(starts, &mirrorv1.Offset{TopicId: d.topic[:], Partition: d.index, Offset: d.offset})
 	}
 	needed, img := p.neededInput(ctx, r, starts), p.img.Load()
-	p.keptInput = map[metadata.ID]bool{}
 	full := r.fullNodes()
 	failing := len(r.groups.errs)+len(p.storeErrors) > 0
 	for _, d := range deferred {
@@ -55,7 +59,7 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		}
 		if from, found := needed[d.partitionID]; found && !occupies(t, d.index, full) {
 			d.offset = from
-			p.keptInput[t.ID] = failing || len(p.waits) > 0 || r.groups.topicErrs[t.Name] != nil
+			p.keptInput[t.ID] = p.keptInput[t.ID] || failing || len(p.waits) > 0 || r.groups.topicErrs[t.Name] != nil
 		}
 		allowed = append(allowed, d)
 	}
@@ -93,7 +97,8 @@ func (p *pass) noteKeptInput() {
 	for _, t := range p.copies() {
 		if t.Mirror.GetRetainUntilMs() == whileInputIsKept {
 			p.notes.add(note{kind: kindDeleted, topic: t.Name, message: "the source has deleted records that groups have consumed, " +
-				"and the copy keeps them until the offsets of those groups are copied"})
+				"and the copy keeps them until the offsets of those groups are copied; after a failover, " +
+				"its retention pauses for restore.retention.pause.ms, so watch the disks, or lower that setting once the groups have caught up"})
 		}
 	}
 }

@@ -6,8 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -119,5 +121,38 @@ func TestDeletedInputStaysWhileTheOffsetsInItsTopicAreUnreadable(t *testing.T) {
 		p.wantNote(notes, "ERROR in: cannot read the offsets")
 		p.wantNote(notes, keptNote)
 		p.want(p.allowedStart, "1")
+	})
+}
+
+func TestInputStaysKeptWhileANewLeaderCannotFetch(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.holdOffsets()
+		p.deferInput(2)
+		p.passes()
+		status := p.status
+		p.status = func(s *mirrorv1.PartitionStatus) {
+			status(s)
+			s.DeferredStart, s.FetchedMs = 0, 0
+		}
+		p.wantNote(p.passes(), keptNote)
+	})
+}
+
+func TestAPauseOfRetentionCreatesNoTopic(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		from := &clusterv1.MirrorSourceTopic{Name: "deleted", LeaderEpochs: []int32{0}, RetainUntilMs: new(int64(1))}
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{Mirror: "m", Topic: from}}})
+		p.want(p.image().TopicByName("deleted") == nil, "true")
+	})
+}
+
+func TestACopyThatLagsCountsAsHoldingTheOffsets(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		in, out := p.image().TopicByName("in"), p.image().TopicByName("out")
+		state := proto.CloneOf(out.Partitions[0].Mirror())
+		state.Progress = &clusterv1.MirrorProgress{SyncedMs: 100}
+		p.apply(metadata.MirrorPartitionRecord(out.ID, 0, state))
+		p.want(p.image().OffsetsHeld(in.ID, 100), "false")
+		p.want(p.image().OffsetsHeld(in.ID, 101), "true")
 	})
 }

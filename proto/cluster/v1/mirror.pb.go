@@ -1346,7 +1346,7 @@ type MirrorSourceTopic struct {
 	LeaderEpochs []int32 `protobuf:"varint,3,rep,packed,name=leader_epochs,json=leaderEpochs,proto3" json:"leader_epochs,omitempty"`
 	// Properties that are not listed keep their local values.
 	Configs []*MirrorSourceTopic_Config `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty"`
-	// Absent: MirrorTopic.retain_until_ms keeps its value. It is ignored for a new topic, and below chronik.mirror.version 2.
+	// Absent: MirrorTopic.retain_until_ms keeps its value. It is ignored below chronik.mirror.version 2, and creates no topic.
 	RetainUntilMs *int64 `protobuf:"varint,30,opt,name=retain_until_ms,json=retainUntilMs,proto3,oneof" json:"retain_until_ms,omitempty"`
 	// Partitions that are not listed, or are not being copied, keep their barriers. They are ignored like retain_until_ms.
 	Barriers      []*MirrorBarrier `protobuf:"bytes,31,rep,name=barriers,proto3" json:"barriers,omitempty"`
