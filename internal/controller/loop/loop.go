@@ -3,6 +3,7 @@ package loop
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -269,6 +270,9 @@ func (l *Loop) activate(lead *leadership) bool {
 	if response.GetCode() != 0 {
 		l.log.Error("cannot activate controller", "term", lead.term, "error", response.GetMessage())
 		return false
+	}
+	if len(records) > 0 { // the formation has moved the producer ids further than the image of the activation knows
+		recs = slices.DeleteFunc(recs, func(r *metadatav1.Record) bool { return r.GetProducerIds() != nil })
 	}
 	img, err := l.propose(lead, append(records, recs...))
 	if err == nil {
