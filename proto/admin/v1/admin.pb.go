@@ -14,12 +14,11 @@
 package adminv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2313,73 +2312,70 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var (
-	file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_chronik_admin_v1_admin_proto_msgTypes  = make([]protoimpl.MessageInfo, 23)
-	file_chronik_admin_v1_admin_proto_goTypes   = []any{
-		SetDirectoryStateRequest_State(0),      // 0: chronik.admin.v1.SetDirectoryStateRequest.State
-		(*Request)(nil),                        // 1: chronik.admin.v1.Request
-		(*Response)(nil),                       // 2: chronik.admin.v1.Response
-		(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
-		(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
-		(*DescribeHiddenRequest)(nil),          // 5: chronik.admin.v1.DescribeHiddenRequest
-		(*DescribeHiddenResponse)(nil),         // 6: chronik.admin.v1.DescribeHiddenResponse
-		(*FinishImportRequest)(nil),            // 7: chronik.admin.v1.FinishImportRequest
-		(*Problem)(nil),                        // 8: chronik.admin.v1.Problem
-		(*DescribeTierRequest)(nil),            // 9: chronik.admin.v1.DescribeTierRequest
-		(*DescribeTierResponse)(nil),           // 10: chronik.admin.v1.DescribeTierResponse
-		(*TierUsage)(nil),                      // 11: chronik.admin.v1.TierUsage
-		(*AdoptStoreRequest)(nil),              // 12: chronik.admin.v1.AdoptStoreRequest
-		(*AdoptStoreResponse)(nil),             // 13: chronik.admin.v1.AdoptStoreResponse
-		(*ListNeededLogsRequest)(nil),          // 14: chronik.admin.v1.ListNeededLogsRequest
-		(*ListNeededLogsResponse)(nil),         // 15: chronik.admin.v1.ListNeededLogsResponse
-		(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
-		(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
-		(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
-		nil,                                    // 19: chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
-		(*ListNeededLogsResponse_Replica)(nil), // 20: chronik.admin.v1.ListNeededLogsResponse.Replica
-		nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-		nil,                                    // 22: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-		(*ReplaceDiskResponse_Disk)(nil),       // 23: chronik.admin.v1.ReplaceDiskResponse.Disk
-		(*BackupStatusRequest)(nil),            // 24: chronik.admin.v1.BackupStatusRequest
-		(*CreateBackupRequest)(nil),            // 25: chronik.admin.v1.CreateBackupRequest
-		(*ListBackupsRequest)(nil),             // 26: chronik.admin.v1.ListBackupsRequest
-		(*DeleteBackupRequest)(nil),            // 27: chronik.admin.v1.DeleteBackupRequest
-		(*RestoreTopicRequest)(nil),            // 28: chronik.admin.v1.RestoreTopicRequest
-		(*DescribeRestoresRequest)(nil),        // 29: chronik.admin.v1.DescribeRestoresRequest
-		(*SkipLostRequest)(nil),                // 30: chronik.admin.v1.SkipLostRequest
-		(*KeepBackupRequest)(nil),              // 31: chronik.admin.v1.KeepBackupRequest
-		(*ReleaseBackupRequest)(nil),           // 32: chronik.admin.v1.ReleaseBackupRequest
-		(*DeleteClusterBackupsRequest)(nil),    // 33: chronik.admin.v1.DeleteClusterBackupsRequest
-		(*ListRestoredStatesRequest)(nil),      // 34: chronik.admin.v1.ListRestoredStatesRequest
-		(*CreateMirrorRequest)(nil),            // 35: chronik.admin.v1.CreateMirrorRequest
-		(*AlterMirrorRequest)(nil),             // 36: chronik.admin.v1.AlterMirrorRequest
-		(*DeleteMirrorRequest)(nil),            // 37: chronik.admin.v1.DeleteMirrorRequest
-		(*ChangeMirrorRequest)(nil),            // 38: chronik.admin.v1.ChangeMirrorRequest
-		(*DescribeMirrorsRequest)(nil),         // 39: chronik.admin.v1.DescribeMirrorsRequest
-		(*DescribeCutoversRequest)(nil),        // 40: chronik.admin.v1.DescribeCutoversRequest
-		(*ReverseMirrorRequest)(nil),           // 41: chronik.admin.v1.ReverseMirrorRequest
-		(*ResyncMirrorRequest)(nil),            // 42: chronik.admin.v1.ResyncMirrorRequest
-		(*InspectSourceRequest)(nil),           // 43: chronik.admin.v1.InspectSourceRequest
-		(*ReadSourceRequest)(nil),              // 44: chronik.admin.v1.ReadSourceRequest
-		(*UndoCutoverRequest)(nil),             // 45: chronik.admin.v1.UndoCutoverRequest
-		(*RestoreTopicResponse)(nil),           // 46: chronik.admin.v1.RestoreTopicResponse
-		(*DescribeRestoresResponse)(nil),       // 47: chronik.admin.v1.DescribeRestoresResponse
-		(*ListRestoredStatesResponse)(nil),     // 48: chronik.admin.v1.ListRestoredStatesResponse
-		(*BackupStatusResponse)(nil),           // 49: chronik.admin.v1.BackupStatusResponse
-		(*CreateBackupResponse)(nil),           // 50: chronik.admin.v1.CreateBackupResponse
-		(*ListBackupsResponse)(nil),            // 51: chronik.admin.v1.ListBackupsResponse
-		(*DeleteClusterBackupsResponse)(nil),   // 52: chronik.admin.v1.DeleteClusterBackupsResponse
-		(*CreateMirrorResponse)(nil),           // 53: chronik.admin.v1.CreateMirrorResponse
-		(*DescribeMirrorsResponse)(nil),        // 54: chronik.admin.v1.DescribeMirrorsResponse
-		(*DescribeCutoversResponse)(nil),       // 55: chronik.admin.v1.DescribeCutoversResponse
-		(*ReverseMirrorResponse)(nil),          // 56: chronik.admin.v1.ReverseMirrorResponse
-		(*ResyncMirrorResponse)(nil),           // 57: chronik.admin.v1.ResyncMirrorResponse
-		(*InspectSourceResponse)(nil),          // 58: chronik.admin.v1.InspectSourceResponse
-		(*ReadSourceResponse)(nil),             // 59: chronik.admin.v1.ReadSourceResponse
-	}
-)
-
+var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_chronik_admin_v1_admin_proto_goTypes = []any{
+	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
+	(*Request)(nil),                        // 1: chronik.admin.v1.Request
+	(*Response)(nil),                       // 2: chronik.admin.v1.Response
+	(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
+	(*DescribeHiddenRequest)(nil),          // 5: chronik.admin.v1.DescribeHiddenRequest
+	(*DescribeHiddenResponse)(nil),         // 6: chronik.admin.v1.DescribeHiddenResponse
+	(*FinishImportRequest)(nil),            // 7: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                        // 8: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),            // 9: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),           // 10: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                      // 11: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),              // 12: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),             // 13: chronik.admin.v1.AdoptStoreResponse
+	(*ListNeededLogsRequest)(nil),          // 14: chronik.admin.v1.ListNeededLogsRequest
+	(*ListNeededLogsResponse)(nil),         // 15: chronik.admin.v1.ListNeededLogsResponse
+	(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
+	(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
+	nil,                                    // 19: chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+	(*ListNeededLogsResponse_Replica)(nil), // 20: chronik.admin.v1.ListNeededLogsResponse.Replica
+	nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	nil,                                    // 22: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	(*ReplaceDiskResponse_Disk)(nil),       // 23: chronik.admin.v1.ReplaceDiskResponse.Disk
+	(*BackupStatusRequest)(nil),            // 24: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 25: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 26: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 27: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 28: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 29: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 30: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 31: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 32: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 33: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*ListRestoredStatesRequest)(nil),      // 34: chronik.admin.v1.ListRestoredStatesRequest
+	(*CreateMirrorRequest)(nil),            // 35: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 36: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 37: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 38: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 39: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 40: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 41: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 42: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 43: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 44: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 45: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 46: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 47: chronik.admin.v1.DescribeRestoresResponse
+	(*ListRestoredStatesResponse)(nil),     // 48: chronik.admin.v1.ListRestoredStatesResponse
+	(*BackupStatusResponse)(nil),           // 49: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 50: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 51: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 52: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 53: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 54: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 55: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 56: chronik.admin.v1.ReverseMirrorResponse
+	(*ResyncMirrorResponse)(nil),           // 57: chronik.admin.v1.ResyncMirrorResponse
+	(*InspectSourceResponse)(nil),          // 58: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 59: chronik.admin.v1.ReadSourceResponse
+}
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	9,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest

@@ -9,13 +9,12 @@
 package adminv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -1062,26 +1061,23 @@ func file_chronik_admin_v1_restore_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_restore_proto_rawDescData
 }
 
-var (
-	file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
-	file_chronik_admin_v1_restore_proto_goTypes  = []any{
-		(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
-		(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
-		(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
-		(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
-		(*ListRestoredStatesRequest)(nil),   // 4: chronik.admin.v1.ListRestoredStatesRequest
-		(*ListRestoredStatesResponse)(nil),  // 5: chronik.admin.v1.ListRestoredStatesResponse
-		(*RestoredState)(nil),               // 6: chronik.admin.v1.RestoredState
-		(*TopicRestore)(nil),                // 7: chronik.admin.v1.TopicRestore
-		(*PartitionRestore)(nil),            // 8: chronik.admin.v1.PartitionRestore
-		(*LostRange)(nil),                   // 9: chronik.admin.v1.LostRange
-		(*SkipLostRequest)(nil),             // 10: chronik.admin.v1.SkipLostRequest
-		(*RestoreTopicResponse_Offset)(nil), // 11: chronik.admin.v1.RestoreTopicResponse.Offset
-		(*SkipLostRequest_Partition)(nil),   // 12: chronik.admin.v1.SkipLostRequest.Partition
-		(*v1.MirrorBarrier)(nil),            // 13: chronik.cluster.v1.MirrorBarrier
-	}
-)
-
+var file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_chronik_admin_v1_restore_proto_goTypes = []any{
+	(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
+	(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
+	(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
+	(*ListRestoredStatesRequest)(nil),   // 4: chronik.admin.v1.ListRestoredStatesRequest
+	(*ListRestoredStatesResponse)(nil),  // 5: chronik.admin.v1.ListRestoredStatesResponse
+	(*RestoredState)(nil),               // 6: chronik.admin.v1.RestoredState
+	(*TopicRestore)(nil),                // 7: chronik.admin.v1.TopicRestore
+	(*PartitionRestore)(nil),            // 8: chronik.admin.v1.PartitionRestore
+	(*LostRange)(nil),                   // 9: chronik.admin.v1.LostRange
+	(*SkipLostRequest)(nil),             // 10: chronik.admin.v1.SkipLostRequest
+	(*RestoreTopicResponse_Offset)(nil), // 11: chronik.admin.v1.RestoreTopicResponse.Offset
+	(*SkipLostRequest_Partition)(nil),   // 12: chronik.admin.v1.SkipLostRequest.Partition
+	(*v1.MirrorBarrier)(nil),            // 13: chronik.cluster.v1.MirrorBarrier
+}
 var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
 	7,  // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
 	11, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset

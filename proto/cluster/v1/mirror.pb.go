@@ -9,12 +9,11 @@
 package clusterv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -3063,49 +3062,46 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_mirror_proto_rawDescData
 }
 
-var (
-	file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-	file_chronik_cluster_v1_mirror_proto_msgTypes  = make([]protoimpl.MessageInfo, 31)
-	file_chronik_cluster_v1_mirror_proto_goTypes   = []any{
-		MirrorState(0),                     // 0: chronik.cluster.v1.MirrorState
-		MirrorPhase(0),                     // 1: chronik.cluster.v1.MirrorPhase
-		MirrorOffsetsAhead_Exemption(0),    // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
-		ChangeMirror_Action(0),             // 3: chronik.cluster.v1.ChangeMirror.Action
-		MirrorFindings_Check(0),            // 4: chronik.cluster.v1.MirrorFindings.Check
-		(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
-		(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
-		(*MirrorCutover)(nil),              // 7: chronik.cluster.v1.MirrorCutover
-		(*MirrorOffsetsAhead)(nil),         // 8: chronik.cluster.v1.MirrorOffsetsAhead
-		(*MirrorPoint)(nil),                // 9: chronik.cluster.v1.MirrorPoint
-		(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
-		(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
-		(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
-		(*MirrorKept)(nil),                 // 13: chronik.cluster.v1.MirrorKept
-		(*MirrorUndone)(nil),               // 14: chronik.cluster.v1.MirrorUndone
-		(*PutMirror)(nil),                  // 15: chronik.cluster.v1.PutMirror
-		(*DeleteMirror)(nil),               // 16: chronik.cluster.v1.DeleteMirror
-		(*MirrorSourceTopic)(nil),          // 17: chronik.cluster.v1.MirrorSourceTopic
-		(*MirrorBarrier)(nil),              // 18: chronik.cluster.v1.MirrorBarrier
-		(*SyncMirrorTopic)(nil),            // 19: chronik.cluster.v1.SyncMirrorTopic
-		(*ChangeMirror)(nil),               // 20: chronik.cluster.v1.ChangeMirror
-		(*FinishPromotion)(nil),            // 21: chronik.cluster.v1.FinishPromotion
-		(*SetOffsetsAhead)(nil),            // 22: chronik.cluster.v1.SetOffsetsAhead
-		(*MirrorFindings)(nil),             // 23: chronik.cluster.v1.MirrorFindings
-		(*SetMirrorFindings)(nil),          // 24: chronik.cluster.v1.SetMirrorFindings
-		(*ReverseMirrorTopic)(nil),         // 25: chronik.cluster.v1.ReverseMirrorTopic
-		(*ReportMirror)(nil),               // 26: chronik.cluster.v1.ReportMirror
-		(*MirrorCutover_Partition)(nil),    // 27: chronik.cluster.v1.MirrorCutover.Partition
-		(*MirrorSourceTopic_Config)(nil),   // 28: chronik.cluster.v1.MirrorSourceTopic.Config
-		(*SetOffsetsAhead_Topic)(nil),      // 29: chronik.cluster.v1.SetOffsetsAhead.Topic
-		(*MirrorFindings_Note)(nil),        // 30: chronik.cluster.v1.MirrorFindings.Note
-		(*MirrorFindings_LateWrites)(nil),  // 31: chronik.cluster.v1.MirrorFindings.LateWrites
-		(*MirrorFindings_LowestEnd)(nil),   // 32: chronik.cluster.v1.MirrorFindings.LowestEnd
-		(*MirrorFindings_Incarnation)(nil), // 33: chronik.cluster.v1.MirrorFindings.Incarnation
-		(*ReportMirror_Partition)(nil),     // 34: chronik.cluster.v1.ReportMirror.Partition
-		(*ReportMirror_Aborting)(nil),      // 35: chronik.cluster.v1.ReportMirror.Aborting
-	}
-)
-
+var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
+	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
+	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
+	(MirrorOffsetsAhead_Exemption)(0),  // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+	(ChangeMirror_Action)(0),           // 3: chronik.cluster.v1.ChangeMirror.Action
+	(MirrorFindings_Check)(0),          // 4: chronik.cluster.v1.MirrorFindings.Check
+	(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
+	(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
+	(*MirrorCutover)(nil),              // 7: chronik.cluster.v1.MirrorCutover
+	(*MirrorOffsetsAhead)(nil),         // 8: chronik.cluster.v1.MirrorOffsetsAhead
+	(*MirrorPoint)(nil),                // 9: chronik.cluster.v1.MirrorPoint
+	(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
+	(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
+	(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
+	(*MirrorKept)(nil),                 // 13: chronik.cluster.v1.MirrorKept
+	(*MirrorUndone)(nil),               // 14: chronik.cluster.v1.MirrorUndone
+	(*PutMirror)(nil),                  // 15: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),               // 16: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),          // 17: chronik.cluster.v1.MirrorSourceTopic
+	(*MirrorBarrier)(nil),              // 18: chronik.cluster.v1.MirrorBarrier
+	(*SyncMirrorTopic)(nil),            // 19: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),               // 20: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),            // 21: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),            // 22: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),             // 23: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),          // 24: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),         // 25: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),               // 26: chronik.cluster.v1.ReportMirror
+	(*MirrorCutover_Partition)(nil),    // 27: chronik.cluster.v1.MirrorCutover.Partition
+	(*MirrorSourceTopic_Config)(nil),   // 28: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),      // 29: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),        // 30: chronik.cluster.v1.MirrorFindings.Note
+	(*MirrorFindings_LateWrites)(nil),  // 31: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*MirrorFindings_LowestEnd)(nil),   // 32: chronik.cluster.v1.MirrorFindings.LowestEnd
+	(*MirrorFindings_Incarnation)(nil), // 33: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 34: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 35: chronik.cluster.v1.ReportMirror.Aborting
+}
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
 	8,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead

@@ -9,12 +9,11 @@
 package mirrorv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1522,34 +1521,31 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_mirror_proto_rawDescData
 }
 
-var (
-	file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-	file_chronik_mirror_v1_mirror_proto_msgTypes  = make([]protoimpl.MessageInfo, 19)
-	file_chronik_mirror_v1_mirror_proto_goTypes   = []any{
-		SchemaStatus_State(0),                 // 0: chronik.mirror.v1.SchemaStatus.State
-		SyncStatus_Note_Kind(0),               // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-		(*FollowStartsRequest)(nil),           // 2: chronik.mirror.v1.FollowStartsRequest
-		(*FollowStartsResponse)(nil),          // 3: chronik.mirror.v1.FollowStartsResponse
-		(*FreezeRequest)(nil),                 // 4: chronik.mirror.v1.FreezeRequest
-		(*FreezeResponse)(nil),                // 5: chronik.mirror.v1.FreezeResponse
-		(*EpochEndsRequest)(nil),              // 6: chronik.mirror.v1.EpochEndsRequest
-		(*EpochEndsResponse)(nil),             // 7: chronik.mirror.v1.EpochEndsResponse
-		(*FormerlyCompactedRequest)(nil),      // 8: chronik.mirror.v1.FormerlyCompactedRequest
-		(*FormerlyCompactedResponse)(nil),     // 9: chronik.mirror.v1.FormerlyCompactedResponse
-		(*PreviewSchemasRequest)(nil),         // 10: chronik.mirror.v1.PreviewSchemasRequest
-		(*PreviewSchemasResponse)(nil),        // 11: chronik.mirror.v1.PreviewSchemasResponse
-		(*StatusRequest)(nil),                 // 12: chronik.mirror.v1.StatusRequest
-		(*StatusResponse)(nil),                // 13: chronik.mirror.v1.StatusResponse
-		(*SchemaStatus)(nil),                  // 14: chronik.mirror.v1.SchemaStatus
-		(*PartitionStatus)(nil),               // 15: chronik.mirror.v1.PartitionStatus
-		(*SyncStatus)(nil),                    // 16: chronik.mirror.v1.SyncStatus
-		(*FollowStartsRequest_Partition)(nil), // 17: chronik.mirror.v1.FollowStartsRequest.Partition
-		(*EpochEndsRequest_Partition)(nil),    // 18: chronik.mirror.v1.EpochEndsRequest.Partition
-		(*FormerlyCompactedResponse_Log)(nil), // 19: chronik.mirror.v1.FormerlyCompactedResponse.Log
-		(*SyncStatus_Note)(nil),               // 20: chronik.mirror.v1.SyncStatus.Note
-	}
-)
-
+var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
+	(SchemaStatus_State)(0),               // 0: chronik.mirror.v1.SchemaStatus.State
+	(SyncStatus_Note_Kind)(0),             // 1: chronik.mirror.v1.SyncStatus.Note.Kind
+	(*FollowStartsRequest)(nil),           // 2: chronik.mirror.v1.FollowStartsRequest
+	(*FollowStartsResponse)(nil),          // 3: chronik.mirror.v1.FollowStartsResponse
+	(*FreezeRequest)(nil),                 // 4: chronik.mirror.v1.FreezeRequest
+	(*FreezeResponse)(nil),                // 5: chronik.mirror.v1.FreezeResponse
+	(*EpochEndsRequest)(nil),              // 6: chronik.mirror.v1.EpochEndsRequest
+	(*EpochEndsResponse)(nil),             // 7: chronik.mirror.v1.EpochEndsResponse
+	(*FormerlyCompactedRequest)(nil),      // 8: chronik.mirror.v1.FormerlyCompactedRequest
+	(*FormerlyCompactedResponse)(nil),     // 9: chronik.mirror.v1.FormerlyCompactedResponse
+	(*PreviewSchemasRequest)(nil),         // 10: chronik.mirror.v1.PreviewSchemasRequest
+	(*PreviewSchemasResponse)(nil),        // 11: chronik.mirror.v1.PreviewSchemasResponse
+	(*StatusRequest)(nil),                 // 12: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),                // 13: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),                  // 14: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),               // 15: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),                    // 16: chronik.mirror.v1.SyncStatus
+	(*FollowStartsRequest_Partition)(nil), // 17: chronik.mirror.v1.FollowStartsRequest.Partition
+	(*EpochEndsRequest_Partition)(nil),    // 18: chronik.mirror.v1.EpochEndsRequest.Partition
+	(*FormerlyCompactedResponse_Log)(nil), // 19: chronik.mirror.v1.FormerlyCompactedResponse.Log
+	(*SyncStatus_Note)(nil),               // 20: chronik.mirror.v1.SyncStatus.Note
+}
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
 	17, // 0: chronik.mirror.v1.FollowStartsRequest.partitions:type_name -> chronik.mirror.v1.FollowStartsRequest.Partition
 	18, // 1: chronik.mirror.v1.FreezeRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition

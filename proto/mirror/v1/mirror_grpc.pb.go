@@ -10,7 +10,6 @@ package mirrorv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -149,23 +148,18 @@ type UnimplementedMirrorsServer struct{}
 func (UnimplementedMirrorsServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
 }
-
 func (UnimplementedMirrorsServer) PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewSchemas not implemented")
 }
-
 func (UnimplementedMirrorsServer) FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FormerlyCompacted not implemented")
 }
-
 func (UnimplementedMirrorsServer) EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EpochEnds not implemented")
 }
-
 func (UnimplementedMirrorsServer) Freeze(context.Context, *FreezeRequest) (*FreezeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Freeze not implemented")
 }
-
 func (UnimplementedMirrorsServer) FollowStarts(context.Context, *FollowStartsRequest) (*FollowStartsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FollowStarts not implemented")
 }

@@ -7,12 +7,11 @@
 package mirrorv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1068,27 +1067,24 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var (
-	file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-	file_chronik_mirror_v1_offsets_proto_goTypes  = []any{
-		(*ProgressRequest)(nil),           // 0: chronik.mirror.v1.ProgressRequest
-		(*ProgressResponse)(nil),          // 1: chronik.mirror.v1.ProgressResponse
-		(*ListRequest)(nil),               // 2: chronik.mirror.v1.ListRequest
-		(*ListResponse)(nil),              // 3: chronik.mirror.v1.ListResponse
-		(*RewindRequest)(nil),             // 4: chronik.mirror.v1.RewindRequest
-		(*RewindResponse)(nil),            // 5: chronik.mirror.v1.RewindResponse
-		(*RevertRequest)(nil),             // 6: chronik.mirror.v1.RevertRequest
-		(*RevertResponse)(nil),            // 7: chronik.mirror.v1.RevertResponse
-		(*CopyRequest)(nil),               // 8: chronik.mirror.v1.CopyRequest
-		(*Group)(nil),                     // 9: chronik.mirror.v1.Group
-		(*Offset)(nil),                    // 10: chronik.mirror.v1.Offset
-		(*CopyResponse)(nil),              // 11: chronik.mirror.v1.CopyResponse
-		(*ListResponse_Group)(nil),        // 12: chronik.mirror.v1.ListResponse.Group
-		(*ListResponse_PartialTopic)(nil), // 13: chronik.mirror.v1.ListResponse.PartialTopic
-		(*CopyResponse_Failure)(nil),      // 14: chronik.mirror.v1.CopyResponse.Failure
-	}
-)
-
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
+	(*ProgressRequest)(nil),           // 0: chronik.mirror.v1.ProgressRequest
+	(*ProgressResponse)(nil),          // 1: chronik.mirror.v1.ProgressResponse
+	(*ListRequest)(nil),               // 2: chronik.mirror.v1.ListRequest
+	(*ListResponse)(nil),              // 3: chronik.mirror.v1.ListResponse
+	(*RewindRequest)(nil),             // 4: chronik.mirror.v1.RewindRequest
+	(*RewindResponse)(nil),            // 5: chronik.mirror.v1.RewindResponse
+	(*RevertRequest)(nil),             // 6: chronik.mirror.v1.RevertRequest
+	(*RevertResponse)(nil),            // 7: chronik.mirror.v1.RevertResponse
+	(*CopyRequest)(nil),               // 8: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                     // 9: chronik.mirror.v1.Group
+	(*Offset)(nil),                    // 10: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),              // 11: chronik.mirror.v1.CopyResponse
+	(*ListResponse_Group)(nil),        // 12: chronik.mirror.v1.ListResponse.Group
+	(*ListResponse_PartialTopic)(nil), // 13: chronik.mirror.v1.ListResponse.PartialTopic
+	(*CopyResponse_Failure)(nil),      // 14: chronik.mirror.v1.CopyResponse.Failure
+}
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
 	9,  // 0: chronik.mirror.v1.ProgressResponse.groups:type_name -> chronik.mirror.v1.Group
 	10, // 1: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
