@@ -395,8 +395,9 @@ type boxController struct {
 func newBoxController(t testing.TB) *boxController {
 	c := &boxController{t: t, rnd: rand.New(rand.NewPCG(1, 1))}
 	c.img.Store(metadata.Empty())
-	c.do(&clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "box-cluster-000000000"}}})
+	// As in a real cluster, the first term skips no producer ids.
 	c.do(&clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: &clusterv1.ActivateController{Node: 1, Term: 1}}})
+	c.do(&clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "box-cluster-000000000"}}})
 	return c
 }
 
